@@ -356,9 +356,8 @@ func (t *txn) prune() error {
 		return nil
 	}
 	t.floor = floor
-	var end [8]byte
-	binary.BigEndian.PutUint64(end[:], uint64(floor)<<16)
-	return t.batch.DeleteRange([]byte{spaceRequest}, appendRequestKey(nil, end[:requestTimeBytes]), nil)
+	t.s.gen.layout.floor.Store(floor)
+	return t.batch.DeleteRange([]byte{spaceRequest}, requestsFrom(floor), nil)
 }
 
 func (t *txn) readRequest(id []byte) (storedReply, bool, error) {

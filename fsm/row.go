@@ -128,6 +128,11 @@ func appendRequestKey(dst, id []byte) []byte {
 	return append(append(dst, spaceRequest), id...)
 }
 
+// requestsFrom is the place at which the request ids of a time in Unix milliseconds begin.
+func requestsFrom(ms int64) []byte {
+	return binary.BigEndian.AppendUint64([]byte{spaceRequest}, uint64(ms)<<16)[:1+requestTimeBytes]
+}
+
 // prefixEnd returns the first key after every key with the prefix. The prefix
 // is a row key, whose first byte is not 0xff, so there is one.
 func prefixEnd(prefix []byte) []byte {

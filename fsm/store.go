@@ -12,7 +12,6 @@ import (
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
@@ -30,12 +29,6 @@ const (
 const (
 	defaultCacheBytes    = 64 << 20
 	defaultMemTableBytes = 32 << 20
-	memTables            = 4 // one that is written to, and those that wait for the disk
-	bloomBitsPerKey      = 10
-
-	// formatVersion pins the on-disk format, so that a newer library does not
-	// write what the previous release of this program cannot read.
-	formatVersion = pebble.FormatTableFormatV6
 )
 
 // ErrClosed is returned by a store that was closed.
@@ -254,14 +247,18 @@ type generation struct {
 	name   string
 	db     *pebble.DB
 	rows   *rowCache
+	layout layout
 	refs   atomic.Int64
 	remove atomic.Bool
 }
 
 func (s *Store) openGeneration(name string, fresh bool) (*generation, error) {
-	o := databaseOptions(s.fs, s.cache, databaseLogger{s.logger, s.halt})
+	o := databaseOptions(bufferedTables{s.fs}, s.cache, databaseLogger{s.logger, s.halt})
 	o.ErrorIfExists = fresh
 	o.MemTableSize = s.memTable
+	o.LBaseMaxBytes = baseMemTables * int64(s.memTable) // #nosec G115 -- small
+	g := &generation{store: s, name: name, rows: newRowCache(s.rowBytes)}
+	o.Experimental.SpanPolicyFunc = g.layout.span
 	var once sync.Once // the engine tries again, as fast as it can
 	o.EventListener = &pebble.EventListener{DataCorruption: s.damaged, BackgroundError: func(err error) {
 		if errors.Is(err, os.ErrNotExist) {
@@ -272,25 +269,9 @@ func (s *Store) openGeneration(name string, fresh bool) (*generation, error) {
 	if err != nil {
 		return nil, err
 	}
-	g := &generation{store: s, name: name, db: db, rows: newRowCache(s.rowBytes)}
+	g.db = db
 	g.refs.Store(1)
 	return g, nil
-}
-
-func databaseOptions(fs vfs.FS, cache *pebble.Cache, logger pebble.Logger) *pebble.Options {
-	o := &pebble.Options{
-		FS:                          fs,
-		Cache:                       cache,
-		DisableWAL:                  true, // the Raft log is the write-ahead log
-		FormatMajorVersion:          formatVersion,
-		MemTableStopWritesThreshold: memTables,
-		Logger:                      logger,
-	}
-	for i := range o.Levels {
-		o.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBitsPerKey)
-		o.Levels[i].FilterType = pebble.TableFilter
-	}
-	return o
 }
 
 func (g *generation) acquire() { g.refs.Add(1) }
