@@ -86,6 +86,15 @@ func (c *Cache[V]) Get(key []byte) (value V, ok bool) {
 	return value, false
 }
 
+// Has reports whether a key has a value. It does not count as a use.
+func (c *Cache[V]) Has(key string) bool {
+	hash := c.Hash(key)
+	s := c.shard(hash)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return find(s.chain(hash).Load(), hash, key) != nil
+}
+
 // Put gives a key a value of so many bytes. An entry that is larger than a shard is not
 // kept, and neither is the one before it.
 func (c *Cache[V]) Put(key string, value V, size int) {
@@ -138,12 +147,17 @@ func (s *shard[V]) putLocked(e *entry[V]) {
 
 // removeLocked takes a key's entry out, if it is at from or behind it in its chain.
 func (s *shard[V]) removeLocked(from *entry[V], hash uint64, key string) {
-	for ; from != nil; from = from.next.Load() {
-		if from.hash == hash && from.key == key {
-			s.dropLocked(from)
-			return
-		}
+	if e := find(from, hash, key); e != nil {
+		s.dropLocked(e)
 	}
+}
+
+// find returns a key's entry, if it is at from or behind it in its chain.
+func find[V any](from *entry[V], hash uint64, key string) *entry[V] {
+	for from != nil && (from.hash != hash || from.key != key) {
+		from = from.next.Load()
+	}
+	return from
 }
 
 // dropLocked takes an entry out of its chain and the ring, where the last one takes its

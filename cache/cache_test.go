@@ -52,6 +52,9 @@ func TestGetWhatWasPut(t *testing.T) {
 	}
 	c.Remove(key(1))
 	c.Remove(key(1))
+	if c.Has(key(1)) || !c.Has(key(2)) {
+		t.Error("Has disagrees with what was put and removed")
+	}
 	if n := count(t, c, 0, 1000); n != 999 {
 		t.Errorf("%d entries are left", n)
 	}

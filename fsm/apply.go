@@ -42,7 +42,7 @@ func (s *Store) ApplyBatch(entries []Entry) []Result {
 	defer func() { _ = t.close() }() // of what was committed, or is given up
 	for i := range entries {
 		r, err := t.apply(&entries[i])
-		if err == nil && t.batch.Len() > groupBytes {
+		if err == nil && t.batch.Len()+t.pending.bytes > groupBytes {
 			err = t.commit()
 		}
 		if err != nil {
@@ -58,10 +58,9 @@ func (s *Store) ApplyBatch(entries []Entry) []Result {
 	return results
 }
 
-// txn gathers the effects of a group of entries in one batch. Rows that the
-// batch changed or read are known by the overlay, since changes cannot be read
-// back from the batch, except for a command that removes a prefix: that one has
-// an indexed batch of its own, which can be read.
+// txn gathers the effects of a group of entries in one batch. Changed rows are pending
+// until the batch is committed, since they cannot be read back from it. A command that
+// removes a prefix has an indexed batch of its own instead, which can be read.
 type txn struct {
 	s     *Store
 	batch *pebble.Batch
@@ -71,11 +70,9 @@ type txn struct {
 	probe  *pebble.Iterator
 	direct bool // the batch is indexed, and is read instead
 	dirty  bool // the batch holds something
-	// scratch has the overlay, its changes in order, and the replies to the requests whose ids
-	// the batch adds.
+	// scratch has the pending rows and the request ids that the batch adds.
 	*scratch
 
-	ids []storedID
 	// floor is the time in Unix milliseconds below which the batch removes ids.
 	floor int64
 
@@ -85,13 +82,6 @@ type txn struct {
 	watched []*watch
 	// passing are the events of all entries.
 	passing []Event
-	buf     []byte
-}
-
-// change is a row that the batch puts or, without a version, deletes.
-type change struct {
-	key string
-	row Row
 }
 
 type storedReply struct {
@@ -99,30 +89,8 @@ type storedReply struct {
 	reply []byte
 }
 
-// scratch is what groups of entries use one after the other: they are applied by one goroutine.
-type scratch struct {
-	overlay  map[string]Row
-	requests map[string]storedReply
-	changes  []change
-}
-
-// mostScratch bounds what is kept of a large group.
-const mostScratch = 4096
-
-// tidy empties it for the next group.
-func (s *scratch) tidy() {
-	if s.overlay == nil || len(s.overlay) > mostScratch {
-		*s = scratch{overlay: make(map[string]Row), requests: make(map[string]storedReply)}
-		return
-	}
-	clear(s.overlay)
-	clear(s.requests)
-	clear(s.changes)
-	s.changes = s.changes[:0]
-}
-
 func (s *Store) newTxn() *txn {
-	s.scratch.tidy()
+	s.scratch.shrink()
 	return &txn{s: s, scratch: &s.scratch, batch: s.gen.db.NewBatch(), floor: s.requests.floor, at: s.at, indexed: s.indexed}
 }
 
@@ -143,25 +111,15 @@ func (t *txn) commit() error {
 	if err := t.keepChanges(); err != nil {
 		return err
 	}
-	t.writeThrough()
+	if err := t.writePending(); err != nil {
+		return err
+	}
 	if err := t.batch.Commit(pebble.NoSync); err != nil {
 		return err
 	}
 	t.s.requests.add(t.ids, t.floor)
 	t.s.at, t.s.indexed = t.at, t.indexed
 	return t.begin(false)
-}
-
-// writeThrough tells the cache of rows what the batch changes.
-func (t *txn) writeThrough() {
-	if t.direct {
-		t.s.gen.rows.forget(t.at.index)
-		return
-	}
-	for i := range t.changes {
-		c := &t.changes[i]
-		t.s.gen.rows.write(c.key, c.row, c.row.Version != 0, t.at.index)
-	}
 }
 
 // begin replaces the batch, which was committed, by an empty one.
@@ -171,7 +129,6 @@ func (t *txn) begin(direct bool) error {
 	}
 	t.direct, t.dirty = direct, false
 	t.tidy()
-	t.ids = nil
 	if direct {
 		t.batch = t.s.gen.db.NewIndexedBatch()
 	} else {
@@ -236,7 +193,7 @@ func (t *txn) apply(e *Entry) (Result, error) {
 	if len(e.Data) > MaxCommandBytes {
 		return Result{Code: Invalid, Index: e.Index}, t.advance(e, 0)
 	}
-	cmd, err := Decode(e.Data)
+	cmd, err := t.decoder.decode(e.Data)
 	if err != nil {
 		return Result{}, err
 	}
@@ -326,7 +283,7 @@ func (r Result) at(e *Entry) Result {
 func (t *txn) remembered(id []byte) (r Result, done bool, err error) {
 	ms := requestTime(id)
 	if ms >= t.floor {
-		prior, ok := t.requests[string(id)]
+		prior, ok := t.requests[requestID(id)]
 		known := ok
 		if !known {
 			prior, ok, known = t.s.requests.find(id, ms)
@@ -373,11 +330,10 @@ func (t *txn) readRequest(id []byte) (storedReply, bool, error) {
 
 func (t *txn) remember(id, reply []byte) error {
 	prior := storedReply{index: t.at.index, reply: reply}
-	k := string(id)
-	t.requests[k] = prior
-	t.ids = append(t.ids, storedID{k, prior})
-	t.buf = appendRequestKey(t.buf[:0], id)
-	return t.batch.Set(t.buf, prior.append(nil), nil)
+	t.requests[requestID(id)] = prior
+	t.ids = append(t.ids, storedID{requestID(id), prior})
+	t.buf = prior.append(appendRequestKey(t.buf[:0], id))
+	return t.batch.Set(t.buf[:1+len(id)], t.buf[1+len(id):], nil)
 }
 
 func (p storedReply) append(dst []byte) []byte {
@@ -403,25 +359,25 @@ func (t *txn) holds(c *fsmpb.Check) (bool, error) {
 	return row.Version == c.GetVersion(), nil
 }
 
-// lookup returns a row without its value, as the entries before left it. The
+// lookup returns a row as the entries before left it; its value may be missing. The
 // version of an absent row is 0.
 func (t *txn) lookup(key []byte) (Row, bool, error) {
-	if row, hit := t.overlay[string(key)]; hit {
+	if row, known := t.known(key); known {
 		return row, row.Version != 0, nil
 	}
 	var row Row
-	if !t.direct {
-		if row, ok, known := t.s.gen.rows.get(key, t.at.index); known {
-			return row, ok, nil
-		}
-	}
+	// Commands rest on the same few rows, which a node that serves no reads would
+	// otherwise search for in every batch.
+	keep := !t.direct
 	found, err := t.stored(key, func(value []byte) (err error) {
-		row, err = parseRow(value)
-		row.Owner, row.Value = bytes.Clone(row.Owner), nil
+		if row, err = parseRow(value); len(value) > maxKeptBytes {
+			row.Value, keep = nil, false
+		}
+		row = row.clone()
 		return err
 	})
-	if err == nil {
-		t.note(key, row) // the commands of a batch rest on the same few rows
+	if err == nil && keep {
+		t.s.gen.rows.keep(string(key), row, found, t.s.at.index)
 	}
 	return row, found, err
 }
@@ -455,20 +411,14 @@ func (t *txn) put(key []byte, row Row) error {
 	if err := t.eachIndexKey(key, row, t.setEmpty); err != nil {
 		return err
 	}
-	t.buf = appendRow(t.buf[:0], row)
-	if err := t.batch.Set(key, t.buf, nil); err != nil {
-		return err
-	}
-	t.change(key, row)
-	return nil
+	return t.change(key, row)
 }
 
 func (t *txn) delete(key []byte) error {
 	if err := t.unindex(key); err != nil {
 		return err
 	}
-	t.change(key, Row{})
-	return t.batch.Delete(key, nil)
+	return t.change(key, Row{})
 }
 
 // deletePrefix removes the rows whose key has the prefix, with their entries
@@ -534,24 +484,6 @@ func (t *txn) eachIndexKey(key []byte, row Row, fn func([]byte) error) error {
 
 func (t *txn) setEmpty(key []byte) error  { return t.batch.Set(key, nil, nil) }
 func (t *txn) deleteKey(key []byte) error { return t.batch.Delete(key, nil) }
-
-// note tells the overlay how a row stands, if the batch cannot be read back.
-func (t *txn) note(key []byte, row Row) {
-	if !t.direct {
-		t.overlay[string(key)] = row
-	}
-}
-
-// change notes a row that the batch changes.
-func (t *txn) change(key []byte, row Row) {
-	if t.direct {
-		return
-	}
-	k := string(key)
-	t.changes = append(t.changes, change{k, row})
-	row.Value = nil
-	t.overlay[k] = row
-}
 
 func removesPrefix(cmd *fsmpb.Command) bool {
 	for _, w := range cmd.GetWrites() {

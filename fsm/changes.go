@@ -146,21 +146,12 @@ func (t *txn) watch(w *fsmpb.Write) error {
 			continue
 		}
 		put := w.GetOp() == fsmpb.Write_PUT
-		if put && t.remembers(key) {
-			return nil
+		if row, _ := t.known(key); put && row.Version != 0 {
+			return nil // it was there
 		}
 		t.changed(one, key[n:], put)
 	}
 	return nil
-}
-
-// remembers reports whether a row is known to be there without a look at the disk.
-func (t *txn) remembers(key []byte) bool {
-	if row, hit := t.overlay[string(key)]; hit || t.direct {
-		return row.Version != 0
-	}
-	_, ok, known := t.s.gen.rows.get(key, t.at.index)
-	return known && ok
 }
 
 func (t *txn) changed(w *watch, rest []byte, put bool) {

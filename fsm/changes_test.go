@@ -62,6 +62,7 @@ func TestChangesBelowWatchedPrefixes(t *testing.T) {
 
 	do(put("dir/a", "1"))                          // 1
 	do(watching("dir/", 1), watching("dir/b/", 1)) // 2
+	get(t, s, "dir/a")                             // a put of a row that was read lately is no change
 	do(put("dir/a", "2"), put("dir/b/c", "1"), put("other", "1"))
 	do(remove(fsmpb.Write_DELETE, "dir/a"), put("dir/a", "3"))
 	do(remove(fsmpb.Write_DELETE_PREFIX, "dir/b/"))

@@ -117,8 +117,10 @@ func Encode(cmd *fsmpb.Command) ([]byte, error) {
 
 // Decode parses a command as Encode made it. An error means that this version
 // cannot know what the command asks for. The command shares the bytes of data.
-func Decode(data []byte) (*fsmpb.Command, error) {
-	cmd := decodeTransaction(data)
+func Decode(data []byte) (*fsmpb.Command, error) { return new(decoder).decode(data) }
+
+func (d *decoder) decode(data []byte) (*fsmpb.Command, error) {
+	cmd := d.transaction(data)
 	known := cmd != nil
 	if !known {
 		cmd = new(fsmpb.Command)

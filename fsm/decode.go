@@ -1,6 +1,8 @@
 package fsm
 
 import (
+	"slices"
+
 	"google.golang.org/protobuf/encoding/protowire"
 
 	"github.com/coffer-secrets/coffer/fsm/fsmpb"
@@ -60,19 +62,20 @@ func (f *field) next(message *[]byte) bool {
 	return true
 }
 
-// operations are the checks and writes of a command, which are allocated at once.
-type operations struct {
+// decoder parses commands into memory that it uses again: a command is valid until the next.
+type decoder struct {
+	cmd    fsmpb.Command
 	checks []fsmpb.Check
 	writes []fsmpb.Write
 }
 
-// decodeTransaction parses a transaction as Encode makes it. It returns nil for all else, such
+// transaction parses a transaction as Encode makes it. It returns nil for all else, such
 // as a special command or a field that this version does not know: the library parses that. The
 // command shares the bytes of data.
 //
 // Every replica parses every command. The library copies each field and allocates each
 // operation, which cost a fifth of what it takes to apply a command.
-func decodeTransaction(data []byte) *fsmpb.Command {
+func (d *decoder) transaction(data []byte) *fsmpb.Command {
 	var f field
 	checks, writes := 0, 0
 	for rest := data; len(rest) > 0; {
@@ -89,24 +92,25 @@ func decodeTransaction(data []byte) *fsmpb.Command {
 	if checks+writes > MaxOps {
 		return nil
 	}
-	cmd := new(fsmpb.Command)
-	o := operations{make([]fsmpb.Check, checks), make([]fsmpb.Write, writes)}
-	if checks > 0 {
-		cmd.Checks = make([]*fsmpb.Check, 0, checks)
-	}
-	if writes > 0 {
-		cmd.Writes = make([]*fsmpb.Write, 0, writes)
-	}
+	d.checks, d.writes = zeroed(d.checks, checks), zeroed(d.writes, writes)
+	d.cmd = fsmpb.Command{Checks: slices.Grow(d.cmd.Checks[:0], checks), Writes: slices.Grow(d.cmd.Writes[:0], writes)}
 	for rest := data; len(rest) > 0; {
-		if !f.next(&rest) || !o.add(cmd, &f) {
+		if !f.next(&rest) || !d.add(&f) {
 			return nil
 		}
 	}
-	return cmd
+	return &d.cmd
+}
+
+// zeroed returns n zero values, in the memory of list if they fit.
+func zeroed[T any](list []T, n int) []T {
+	clear(list)
+	return slices.Grow(list[:0], n)[:n]
 }
 
 // add puts a field into a command.
-func (o *operations) add(cmd *fsmpb.Command, f *field) bool {
+func (d *decoder) add(f *field) bool {
+	cmd := &d.cmd
 	switch f.tag {
 	case commandVersion:
 		cmd.Version = uint32(f.number) // #nosec G115 -- what the library makes of it
@@ -117,11 +121,11 @@ func (o *operations) add(cmd *fsmpb.Command, f *field) bool {
 	case commandTime:
 		cmd.Time = int64(f.number) // #nosec G115 -- a negative one is encoded so
 	case commandCheck:
-		c := &o.checks[len(cmd.Checks)]
+		c := &d.checks[len(cmd.Checks)]
 		cmd.Checks = append(cmd.Checks, c)
 		return decodeCheck(c, f.bytes)
 	case commandWrite:
-		w := &o.writes[len(cmd.Writes)]
+		w := &d.writes[len(cmd.Writes)]
 		cmd.Writes = append(cmd.Writes, w)
 		return decodeWrite(w, f.bytes)
 	case commandReply:

@@ -51,7 +51,7 @@
 //
 // # Why not otherwise
 //
-// An indexed batch for every group would make the overlay in txn unnecessary,
+// An indexed batch for every group would make the pending rows of txn unnecessary,
 // and costs more than the rest of applying; it is used only for commands that
 // remove a prefix. Two-phase checks outside the state machine would save
 // decoding, and lose that a conflict is decided once, by the order of the log.

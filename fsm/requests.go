@@ -6,9 +6,9 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// recentRequests is how many request ids are kept in memory at least, if so
-// many were added.
-const recentRequests = 1 << 15
+// recentRequests is how many request ids are kept in memory at least, if so many were added:
+// more than are under way at once, and few enough to stay in the processor's cache.
+const recentRequests = 1 << 12
 
 // requestCache knows all request ids later than a time, so that a fresh one
 // needs no look into the database to be known as such. ApplyBatch alone uses it.
@@ -24,7 +24,7 @@ type requestCache struct {
 }
 
 // requestID and keptReply hold no pointers, so that the garbage collector has nothing
-// to do with tens of thousands of them.
+// to do with thousands of them.
 type requestID [requestIDBytes]byte
 
 // keptReply is the index at which a command was applied, or 0 if that and its reply
@@ -51,7 +51,8 @@ func (c *requestCache) add(ids []storedID, floor int64) {
 	c.floor = max(c.floor, floor)
 	if len(c.young) >= recentRequests {
 		c.before = max(c.before, c.latest[1])
-		c.old, c.young = c.young, nil
+		c.old, c.young = c.young, c.old
+		clear(c.young)
 		c.latest = [2]int64{0, c.latest[0]}
 	}
 	if c.young == nil {
@@ -62,14 +63,14 @@ func (c *requestCache) add(ids []storedID, floor int64) {
 		if len(ids[i].reply.reply) > 0 { // replies are as large as answers: they stay in the database
 			kept = 0
 		}
-		c.young[requestID([]byte(ids[i].id))] = kept
-		c.latest[0] = max(c.latest[0], requestTime([]byte(ids[i].id)))
+		c.young[ids[i].id] = kept
+		c.latest[0] = max(c.latest[0], requestTime(ids[i].id[:]))
 	}
 }
 
 // storedID is a request id and what was answered.
 type storedID struct {
-	id    string
+	id    requestID
 	reply storedReply
 }
 

@@ -65,7 +65,7 @@ func fill(db *pebble.DB, r io.Reader) error {
 	if h.Index == 0 {
 		return malformed("no applied index")
 	}
-	t := &txn{batch: db.NewBatch(), at: state{h.Index, h.Term, h.Time}}
+	t := &txn{scratch: new(scratch), batch: db.NewBatch(), at: state{h.Index, h.Term, h.Time}}
 	defer func() { _ = t.close() }() // of what was committed, or is given up
 	for {
 		key, value, err := in.Next()

@@ -12,8 +12,8 @@ const (
 	rowOverhead  = 64      // of a row beside its bytes
 )
 
-// rowCache keeps rows as they stand after the last change, written through when
-// they change and added when they are read. A skip list of tens of thousands of
+// rowCache keeps rows as they stand after the last change: added when they are read,
+// and replaced when they change. A skip list of tens of thousands of
 // rows costs some microseconds to search, and the same few rows are read for
 // nearly every request.
 //
@@ -69,13 +69,16 @@ func (c *rowCache) keep(key string, row Row, ok bool, index uint64) {
 	c.set(key, keptRow{row, ok, since})
 }
 
-// write replaces a row by what an entry makes of it, before anybody sees that. The row's
+// write replaces a row by what an entry makes of it, before anybody sees that. It adds none:
+// most written rows are not read soon, and would drive out those that are. The row's
 // bytes are those of the entry, of which a cached row would keep all.
 func (c *rowCache) write(key string, row Row, ok bool, index uint64) {
 	s := c.stripe(key)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.changed = index
+	if s.changed = index; !c.rows.Has(key) {
+		return
+	}
 	if n := len(row.Value); n+len(row.Owner) <= maxKeptBytes {
 		own := append(append(make([]byte, 0, n+len(row.Owner)), row.Value...), row.Owner...)
 		row.Value, row.Owner = own[:n:n], own[n:]
