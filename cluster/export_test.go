@@ -33,6 +33,9 @@ func BestTime(stamp int64, told ...PeerTime) int64 {
 	return all.best(stamp)
 }
 
+// SegmentFiles are what a log in raft-wal is written with.
+func SegmentFiles() types.VFS { return segmentFiles() }
+
 // WALLog is a log in raft-wal.
 type WALLog = walLog
 

@@ -243,7 +243,28 @@ func openWALFiles(o walOptions) (*walFiles, error) {
 func (f *walFiles) Close() error { return errors.Join(f.WAL.Close(), f.meta.Close()) }
 
 // segmentFiles are those of the machine.
-func segmentFiles() types.VFS { return walfs.New() }
+func segmentFiles() types.VFS { return appendedFiles{walfs.New()} }
+
+// appendedFiles are segments that are quick to append to.
+type appendedFiles struct{ types.VFS }
+
+// Create implements types.VFS.
+func (f appendedFiles) Create(dir, name string, size uint64) (types.WritableFile, error) {
+	file, err := f.VFS.Create(dir, name, size)
+	if err != nil {
+		return nil, err
+	}
+	return forAppends(file)
+}
+
+// OpenWriter implements types.VFS.
+func (f appendedFiles) OpenWriter(dir, name string) (types.WritableFile, error) {
+	file, err := f.VFS.OpenWriter(dir, name)
+	if err != nil {
+		return nil, err
+	}
+	return forAppends(file)
+}
 
 // privateWALFiles are the files of the log, which the library would let
 // everybody read.
