@@ -3,8 +3,8 @@ package cluster_test
 import (
 	"errors"
 	"slices"
-	"strconv"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -98,24 +98,57 @@ func TestIntake(t *testing.T) {
 	expect("f")
 }
 
-// TestIntakeBounds: no group is larger than what Raft takes without a wait, and with
-// peers nothing waits for a group.
-func TestIntakeBounds(t *testing.T) {
+// groups submits commands at once, and returns the sizes of the groups that are handed on
+// while one after the other is applied, until no time has to pass.
+func groups(in *cluster.Intake, h *handed, commands int) (sizes []int) {
+	for range commands {
+		in.Submit("")
+	}
+	for group := h.taken(); len(group) > 0; group = h.taken() {
+		sizes = append(sizes, len(group))
+		in.Next()
+	}
+	return sizes
+}
+
+// TestIntakeGroups: alone, a group is about half of the callers and no larger than what Raft
+// takes without a wait. A small one waits for more, but only once after a load has ended.
+func TestIntakeGroups(t *testing.T) {
 	t.Parallel()
-	const many = 600
-	for _, alone := range []bool{true, false} {
-		h := newHanded()
-		in := cluster.NewIntake(h.apply, alone)
-		for i := range many {
-			in.Submit(strconv.Itoa(i))
+	synctest.Test(t, func(t *testing.T) {
+		h := newHanded("")
+		defer close(h.outcomes[""])
+		in := cluster.NewIntake(h.apply, true)
+		for i, step := range []struct {
+			commands   int
+			sizes      []int
+			afterAWait int
+		}{
+			{commands: 5, sizes: []int{1, 4}},
+			{commands: 32, sizes: []int{1, 17, 14}},
+			{commands: 32, sizes: []int{14, 17}, afterAWait: 1},
+			{commands: 1, sizes: []int{1}},
+			{commands: 600, sizes: []int{1, 248, 248}, afterAWait: 103},
+		} {
+			sizes := groups(in, h, step.commands)
+			<-time.After(2 * time.Millisecond) // of the bubble
+			if late := len(h.taken()); !slices.Equal(sizes, step.sizes) || late != step.afterAWait {
+				t.Errorf("step %d: groups of %v, and %d commands after a wait", i, sizes, late)
+			}
+			in.Next()
 		}
-		var sizes []int
-		for total := 0; total < many; in.Next() {
-			sizes = append(sizes, len(h.taken()))
-			total += sizes[len(sizes)-1]
-		}
-		if want := []int{1, 248, 248, 103}; alone && !slices.Equal(sizes, want) || !alone && !slices.Equal(sizes, []int{many}) {
-			t.Errorf("alone %v: groups of %v", alone, sizes)
+	})
+}
+
+// TestIntakeWithPeers: nothing waits for a group.
+func TestIntakeWithPeers(t *testing.T) {
+	t.Parallel()
+	h := newHanded("")
+	defer close(h.outcomes[""])
+	in := cluster.NewIntake(h.apply, false)
+	for _, commands := range []int{600, 1} {
+		if sizes := groups(in, h, commands); !slices.Equal(sizes, []int{commands}) {
+			t.Errorf("%d commands: groups of %v", commands, sizes)
 		}
 	}
 }
