@@ -122,7 +122,8 @@ type Sizes struct {
 	// are those of fsm.
 	Cache, MemTable int64
 	// Log is the size of entries after which a snapshot is taken, whatever their number,
-	// and that of those that stay in the log behind it. 0: 16 MiB.
+	// and that of those that stay in the log behind it. 0: 16 MiB. It is half of
+	// the Reserve at most.
 	Log int64
 	// Reserve is how much of the disk is kept free for when it is full; writes are
 	// refused when less is left. 0: none, and a full disk halts the node.

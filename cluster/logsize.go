@@ -23,7 +23,9 @@ const (
 
 // logSize knows how long the end of the log is.
 type logSize struct {
-	limit uint64
+	// most is the limit where the disk has room for it; room is nil if that is not known.
+	most uint64
+	room *space
 	// long says that the entries since the last snapshot are beyond the limit.
 	long chan struct{}
 
@@ -42,11 +44,15 @@ func newLogSize(limit int64) *logSize {
 	if limit <= 0 {
 		limit = defaultLogBytes
 	}
-	return &logSize{limit: uint64(limit), long: make(chan struct{}, 1)}
+	return &logSize{most: uint64(limit), long: make(chan struct{}, 1)}
 }
+
+// limit is the size of entries after which a snapshot is taken, and of those that stay behind it.
+func (s *logSize) limit() uint64 { return s.room.forLog(s.most) }
 
 // add counts entries that are in the log now.
 func (s *logSize) add(entries ...*raft.Log) {
+	limit := s.limit()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, e := range entries {
@@ -55,14 +61,14 @@ func (s *logSize) add(entries ...*raft.Log) {
 		}
 		s.stored += uint64(len(e.Data) + len(e.Extensions))
 		s.last = e.Index
-		if len(s.marks) == 0 || s.stored-s.marks[len(s.marks)-1].stored >= s.limit/logMarks {
+		if len(s.marks) == 0 || s.stored-s.marks[len(s.marks)-1].stored >= limit/logMarks {
 			s.marks = append(s.marks, logMark{e.Index, s.stored})
 		}
 	}
-	for len(s.marks) > 1 && s.stored-s.marks[1].stored > s.limit {
+	for len(s.marks) > 1 && s.stored-s.marks[1].stored > s.most {
 		s.marks = s.marks[1:]
 	}
-	if s.stored-s.cut > s.limit {
+	if s.stored-s.cut > limit {
 		select {
 		case s.long <- struct{}{}:
 		default:
@@ -77,7 +83,7 @@ func (s *logSize) snapshot(most uint64) uint64 {
 	defer s.mu.Unlock()
 	s.cut = s.stored
 	for _, m := range s.marks {
-		if s.stored-m.stored > s.limit {
+		if s.stored-m.stored > s.limit() {
 			continue
 		}
 		if m == s.marks[0] { // all that is known of fits

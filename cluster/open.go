@@ -69,7 +69,7 @@ func (n *opening) open(p parts) (err error) {
 		return err
 	}
 	n.stores.log.snapshots = n.snapshots
-	n.stores.space, n.stores.log.space = room, room
+	n.stores.space, n.stores.log.space, n.stores.log.size.room = room, room, room
 	n.store, err = fsm.Open(fsm.Options{
 		Dir: filepath.Join(c.Dir, StateDir), FS: p.fs, Logger: c.Logger, CacheBytes: c.Sizes.Cache, MemTableBytes: uint64(max(0, c.Sizes.MemTable)), Fatal: n.halt,
 	})

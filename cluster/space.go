@@ -40,6 +40,9 @@ const (
 	spentPart = 4
 	// smallPart is the part of a small disk that is reserved at most.
 	smallPart = 16
+	// logPart is the part of the reserve that the log may grow by until it is cut, and
+	// fullLogPart that on a full disk, where the reserve is all that deletions have.
+	logPart, fullLogPart = 2, 16
 	// growthSlack is by how many bytes the rows of a command may grow on a full disk. What
 	// deletes or revokes often notes that in a row first.
 	growthSlack = 512
@@ -56,6 +59,8 @@ type space struct {
 	logger  *slog.Logger
 	full    atomic.Bool
 	spent   atomic.Bool // the reserve too
+	// fitted is the size of the reserve on this disk; 0: not known.
+	fitted atomic.Uint64
 
 	mu   sync.Mutex // held while the reserve is made or freed
 	held bool
@@ -84,6 +89,7 @@ func (s *space) look() {
 	if usage.TotalBytes > 0 {
 		reserve = min(reserve, usage.TotalBytes/smallPart)
 	}
+	s.fitted.Store(reserve)
 	if s.spent.Load() && free >= 2*reserve/spentPart {
 		s.spent.Store(false)
 		s.logger.Info("there is room to follow the leader again")
@@ -96,6 +102,17 @@ func (s *space) look() {
 	case free >= roomFactor*reserve:
 		s.hold(int64(reserve)) // #nosec G115 -- no more than s.reserve
 	}
+}
+
+// forLog bounds the length of the log by what the disk can spare.
+func (s *space) forLog(most uint64) uint64 {
+	if s == nil || s.fitted.Load() == 0 {
+		return most
+	}
+	if s.full.Load() {
+		return min(most, s.fitted.Load()/fullLogPart)
+	}
+	return min(most, s.fitted.Load()/logPart)
 }
 
 // watched reports whether anybody finds out that there is room again.

@@ -12,6 +12,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/coffer-secrets/coffer/cluster"
 	"github.com/coffer-secrets/coffer/cmd/internal/config"
 	"github.com/coffer-secrets/coffer/cmd/internal/resident"
 )
@@ -61,7 +62,7 @@ type memory struct {
 	heap int64
 	// cache holds blocks and rows of the state, memTable what is not on disk yet.
 	cache, memTable int64
-	// log is what may be in the Raft log since the last snapshot, and behind it.
+	// log is what may be in a Raft log in bolt, which maps it, since the last snapshot and behind it.
 	log int64
 	// bodies are those of all requests that are under way.
 	bodies int64
@@ -74,6 +75,18 @@ func divide(limit int64) memory {
 	}
 	heap := max(limit-fixedMemory, leastHeap)
 	return memory{heap: heap, cache: heap / 9, memTable: min(heap/12, 64<<20), log: min(heap/18, 64<<20), bodies: heap / 6}
+}
+
+// leastWALBytes is that much of a log in raft-wal, which takes no memory. A follower that lacks
+// less gets entries instead of the whole state: under full load, it may stall for a second.
+const leastWALBytes = 32 << 20
+
+// logBytes is what may be in a kind of log store since the last snapshot, and behind it.
+func (m memory) logBytes(store string) int64 {
+	if store == cluster.LogStoreBolt {
+		return m.log
+	}
+	return max(m.log, leastWALBytes)
 }
 
 // available is what the machine has, or the process's control group may use. Where

@@ -203,7 +203,7 @@ func (s *Server) openNode(ctx context.Context) error {
 	opened, err := cluster.Open(cluster.Config{
 		Dir: storage.Path, NodeID: id, Address: clusterHost(s.cfg.ClusterAddr), LogStore: storage.LogStore,
 		Transport: s.peers.port.RaftTransport(), Peers: s.peers.asked(), NoLease: !storage.LeaderLease,
-		Sizes: cluster.Sizes{Cache: memory.cache, MemTable: memory.memTable, Log: memory.log, Reserve: reserve},
+		Sizes: cluster.Sizes{Cache: memory.cache, MemTable: memory.memTable, Log: memory.logBytes(storage.LogStore), Reserve: reserve},
 		Clock: clock, Logger: s.log.Logger, Fatal: func(err error) { s.fatal <- err },
 		SnapshotThreshold: storage.SnapshotThreshold, TrailingLogs: storage.TrailingLogs, SnapshotInterval: storage.SnapshotInterval,
 		ElectionTimeout: time.Duration(max(1, storage.PerformanceMultiplier)) * cluster.DefaultElectionTimeout,
