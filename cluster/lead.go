@@ -30,6 +30,8 @@ type leading struct {
 	term atomic.Uint64
 	// intake is the way of commands to Raft.
 	intake intake
+	// late tells proposers when to look whether anybody still waits for them.
+	late sharedTimer
 	// refusing are commands that a transfer of leadership blocks.
 	refusing refusals
 	voters   atomic.Pointer[voters]

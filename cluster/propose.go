@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -73,21 +74,37 @@ func (n *Node) Propose(ctx context.Context, cmd *fsmpb.Command) (fsm.Result, err
 	return *result, nil
 }
 
-// patience is for how long a caller may be gone before a command is given up for it: most take
-// less, and to wait for the end of a context costs more than all else of waiting.
+// patience is for how long at most a caller may be gone, or the node closed, before a command is
+// given up: most take less, and to watch for either costs more than all else of waiting.
 const patience = 50 * time.Millisecond
 
 // patiently is either for a context, which is asked late.
 func patiently(ctx context.Context, n *Node, done <-chan error) (ended bool, err error) {
 	if at, ok := ctx.Deadline(); !ok || time.Until(at) > patience {
-		late := make(chan struct{})
-		timer := time.AfterFunc(patience, func() { close(late) })
-		defer timer.Stop()
-		if ended, err := n.either(done, late); !ended {
+		select {
+		case err := <-done:
 			return false, err
+		case <-n.leading.late.soon():
 		}
 	}
 	return n.either(done, ctx.Done())
+}
+
+// sharedTimer is one timer of patience for all who wait at about the same time.
+type sharedTimer struct{ expired atomic.Pointer[chan struct{}] }
+
+// soon returns a channel that is closed within patience.
+func (t *sharedTimer) soon() <-chan struct{} {
+	if running := t.expired.Load(); running != nil {
+		return *running
+	}
+	expired := make(chan struct{})
+	t.expired.Store(&expired)
+	time.AfterFunc(patience, func() {
+		t.expired.CompareAndSwap(&expired, nil)
+		close(expired)
+	})
+	return expired
 }
 
 // proposeError sorts the errors of Raft. Those that it answers before an entry

@@ -42,15 +42,15 @@ func (b *Barrier) SealName(prefix []byte, path string) ([]byte, error) {
 	return b.sealName(prefix, path, true)
 }
 
-// SealNameOnce is SealName for what nobody will ask for again, such as a name that is removed.
-// It does not drive others out of the cache.
+// SealNameOnce is SealName for a name that may never be asked for again, such as one that is
+// written or removed. It does not drive others out of the cache.
 func (b *Barrier) SealNameOnce(prefix []byte, path string) ([]byte, error) {
 	return b.sealName(prefix, path, false)
 }
 
 func (b *Barrier) sealName(prefix []byte, path string, keep bool) ([]byte, error) {
-	if err := checkPath(prefix, path); err != nil {
-		return nil, err
+	if len(prefix)+len(path) > MaxSealedName {
+		return nil, ErrNameTooLong
 	}
 	if b.closed.Load() {
 		return nil, ErrSealed
@@ -59,7 +59,10 @@ func (b *Barrier) sealName(prefix []byte, path string, keep bool) ([]byte, error
 	key := cacheKey(buf[:0], prefix, path)
 	head := len(key) - len(path)
 	if sealed, ok := b.sealed.Get(key); ok {
-		return sealed, nil
+		return sealed, nil // it was checked when it was sealed
+	}
+	if err := checkPath(prefix, path); err != nil {
+		return nil, err
 	}
 	b.mu.RLock()
 	defer b.mu.RUnlock()

@@ -104,7 +104,7 @@ func (r *Region) Put(path string, value []byte) error {
 
 // PutRow is Put with what the row shall be indexed by.
 func (r *Region) PutRow(path string, value []byte, opts PutOptions) error {
-	key, err := r.Key(path)
+	key, err := r.key(path, r.tx.store.barrier.SealNameOnce)
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync"
 	"unicode/utf8"
 
 	"github.com/go-json-experiment/json/jsontext"
@@ -50,8 +51,9 @@ func ParseBody(raw []byte, lim Limits) (map[string]json.RawMessage, error) {
 	if members := plainMembers(raw); members != nil {
 		return members, nil
 	}
-	// The decoder reads a bytes.Buffer in place.
-	dec := jsontext.NewDecoder(bytes.NewBuffer(raw))
+	dec := decoders.Get().(*jsontext.Decoder)
+	defer release(dec, len(raw))
+	dec.Reset(bytes.NewBuffer(raw)) // which it reads in place
 	switch dec.PeekKind() {
 	case 'n':
 		if _, err := dec.ReadToken(); err != nil {
@@ -80,6 +82,20 @@ func ParseBody(raw []byte, lim Limits) (map[string]json.RawMessage, error) {
 		return nil, err
 	}
 	return members, nil
+}
+
+// decoders are used again: a new one allocates a dozen times for the names of a small body.
+var decoders = sync.Pool{New: func() any { return new(jsontext.Decoder) }}
+
+// maxPooledBody is the size of a body beyond which its decoder may have grown too large to keep.
+const maxPooledBody = 4 << 10
+
+// release returns a decoder to the pool, without its hold on the body.
+func release(dec *jsontext.Decoder, size int) {
+	if size <= maxPooledBody {
+		dec.Reset(new(bytes.Buffer))
+		decoders.Put(dec)
+	}
 }
 
 // plainMembers reads an object whose members are all strings that stand for themselves, as
