@@ -33,6 +33,8 @@ type options struct {
 	secrets int
 	// growth, if set, measures what up to so many of each thing do to requests instead.
 	growth int
+	// sustain, if set, measures how rates hold under a load of that length instead.
+	sustain time.Duration
 	// profile, if set, is where a profile of the server goes instead.
 	profile string
 	timing  bool
@@ -95,6 +97,7 @@ func parse() (func(context.Context, options) error, options, error) {
 	flag.StringVar(&o.out.markdown, "markdown", "", "write the table to this file")
 	flag.IntVar(&o.secrets, "secrets", 0, "measure what it costs to hold so many secrets, instead of rates")
 	flag.IntVar(&o.growth, "growth", 0, "measure how common requests slow down with up to so many secrets, tokens, entities and others, instead of rates")
+	flag.DurationVar(&o.sustain, "sustain", 0, "load a server for so long without a pause, with writes or each -work, and tell how the rate holds, instead")
 	flag.StringVar(&o.profile, "profile", "", "write a CPU profile of the server under each load to this file, instead of rates, or beside them with -database")
 	flag.BoolVar(&o.timing, "timing", false, "compare how long failed logins take with names that exist and with others, instead of rates")
 	flag.BoolVar(&o.database, "database", false, "measure credentials of a PostgreSQL beside its own CREATE ROLE, and revoking them, instead")
@@ -110,6 +113,8 @@ func parse() (func(context.Context, options) error, options, error) {
 		return measureSize, o, nil
 	case o.growth > 0:
 		return measureGrowth, o, nil
+	case o.sustain != 0:
+		return measureSustained, o, o.check()
 	case o.database:
 		return measureDatabase, o, nil
 	case o.timing:
@@ -138,6 +143,9 @@ func (o *options) check() error {
 	}
 	if len(o.given.addresses) > 0 && (o.tls || o.audit) {
 		return errors.New("-tls and -audit are for servers that this program starts")
+	}
+	if o.sustain != 0 && (o.sustain < time.Second || len(o.given.addresses) > 0 || o.tls || o.audit) {
+		return errors.New("-sustain takes a second or more, and neither -target, -tls nor -audit")
 	}
 	if o.tls && o.nodes > 1 {
 		return errors.New("-tls is for one node")

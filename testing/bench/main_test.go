@@ -85,6 +85,23 @@ func TestEveryWork(t *testing.T) {
 	}
 }
 
+// TestSustain: a long load is told in parts, none of which has an error.
+func TestSustain(t *testing.T) {
+	t.Parallel()
+	s := kit.New(t, kit.Engines(builtin.Engines()...))
+	servers, err := (&given{addresses: []string{s.URL}, tokens: []string{s.Root}}).targets(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	var out strings.Builder
+	if err := sustain(t.Context(), options{conns: []int{2}, sustain: 200 * time.Millisecond}, works()[0], servers[0], &out); err != nil {
+		t.Fatal(err)
+	}
+	if text := out.String(); strings.Count(text, " 0\n") != sustainParts || !strings.Contains(text, " 200ms ") {
+		t.Errorf("it tells:\n%s", text)
+	}
+}
+
 // TestMisuse: what cannot be measured is said before anything is.
 func TestMisuse(t *testing.T) {
 	t.Parallel()
@@ -96,6 +113,7 @@ func TestMisuse(t *testing.T) {
 		"unknown work":   func(o *options) { o.works = []string{"kv v3"} },
 		"TLS of another": func(o *options) { o.tls, o.given.addresses = true, []string{"http://x:1"} },
 		"TLS of three":   func(o *options) { o.tls, o.nodes = true, 3 },
+		"another's load": func(o *options) { o.sustain, o.given.addresses = time.Minute, []string{"http://x:1"} },
 		"no rounds":      func(o *options) { o.rounds = 0 },
 		"no names":       func(o *options) { o.names = 0 },
 	} {

@@ -212,7 +212,7 @@ func (r *rig) tell(w work, conns int, crews []*crew) error {
 			},
 			Errors: got.Errors, Late: got.Late,
 			Memory: c.memory,
-			Floor:  w.floor, FloorRate: floor.Rate, FloorP50: floor.Quantile(0.5).Seconds(), Ratio: got.Rate / floor.Rate, Goal: w.goal,
+			Floor:  w.floor, FloorRate: floor.Rate, FloorP50: floor.Quantile(0.5).Seconds(), Ratio: got.Rate / floor.Rate, Goal: w.goalOf(r.nodes),
 		}
 		if done := len(got.Took) - got.Late; done > 0 {
 			l.CPU = c.used.Seconds() / float64(done)

@@ -26,7 +26,8 @@ var errAbsent = errors.New("not offered")
 type work struct {
 	name  string
 	floor string
-	goal  float64
+	// goal is the part of its floor to reach, and clusterGoal that of several nodes, if it is another.
+	goal, clusterGoal float64
 	// each is how many operations of the floor one of it needs at least.
 	each float64
 	// node is the one that is asked: 0 for the first, which leads.
@@ -34,6 +35,13 @@ type work struct {
 	// profiled says that the compiler is told of it.
 	profiled bool
 	prepare  func(a *admin, conns int) (script, error)
+}
+
+func (w *work) goalOf(nodes int) float64 {
+	if nodes > 1 && w.clusterGoal > 0 {
+		return w.clusterGoal
+	}
+	return w.goal
 }
 
 // The names of the floors.
@@ -59,9 +67,9 @@ const value = `{"data":{"username":"app","password":"Tr0ub4dor&3-and-a-rather-lo
 // works are what can be measured, in order.
 func works() []work {
 	return []work{
-		{name: "kv v2 write", floor: floorRaft, goal: 0.4, profiled: true, prepare: writes},
+		{name: "kv v2 write", floor: floorRaft, goal: 0.6, profiled: true, prepare: writes},
 		{name: "kv v2 write over HTTP", floor: floorProposing, prepare: writes},
-		{name: "kv v2 read", floor: floorHTTP, goal: 0.5, profiled: true, prepare: reads},
+		{name: "kv v2 read", floor: floorHTTP, goal: 0.85, clusterGoal: 0.7, profiled: true, prepare: reads},
 		{name: "http alone", floor: floorPlain, prepare: health},
 		{name: "kv v2 mixed 95/5", floor: floorHTTP, prepare: mixed},
 		{name: "kv v2 cas contention", floor: floorRaft, prepare: contention},
