@@ -1,7 +1,6 @@
 package main
 
 import (
-	"encoding/json"
 	"fmt"
 	"net/http"
 
@@ -38,22 +37,11 @@ func tokenRevoke(a *admin, _ int) (script, error) {
 	create := load.Message(http.MethodPost, "/v1/auth/token/create", a.target.token, newToken)
 	root := a.target.token
 	return func(c *load.Conn, _, _ int) error {
-		status, body, err := c.Ask(create)
+		token, err := madeToken(c, create)
 		if err != nil {
 			return err
 		}
-		if status != http.StatusOK {
-			return &load.StatusError{Status: status, Body: body}
-		}
-		var made struct {
-			Auth struct {
-				Token string `json:"client_token"`
-			} `json:"auth"`
-		}
-		if err := json.Unmarshal(body, &made); err != nil {
-			return err
-		}
-		return c.Do(load.Message(http.MethodPost, "/v1/auth/token/revoke", root, fmt.Sprintf(`{"token":%q}`, made.Auth.Token)), 0)
+		return c.Do(load.Message(http.MethodPost, "/v1/auth/token/revoke", root, fmt.Sprintf(`{"token":%q}`, token)), 0)
 	}, a.err
 }
 

@@ -75,7 +75,7 @@ func parse() (func(context.Context, options) error, options, error) {
 	flag.IntVar(&o.rounds, "rounds", 3, "rounds of each measurement; the median counts")
 	flag.DurationVar(&o.round, "round", 3*time.Second, "length of a round")
 	flag.DurationVar(&o.warmUp, "warm-up", time.Second, fmt.Sprintf("load before the first round, which does not count; %d times as long before the first work", coldStart))
-	flag.IntVar(&o.names, "names", 10000, "how many names a list has")
+	flag.IntVar(&o.names, "names", 10000, "how many names a list has, and how many callers a fleet")
 	flag.Float64Var(&o.rate, "rate", 0, "operations a second to begin, whatever they take (open loop), instead of the next when one is done")
 	flag.Func("work", "which work, with commas; all by default (see -list; with -growth, the things in its table)", func(text string) error {
 		o.works = append(o.works, strings.Split(text, ",")...)

@@ -70,6 +70,7 @@ func works() []work {
 		{name: "kv v2 write", floor: floorRaft, goal: 0.6, profiled: true, prepare: writes},
 		{name: "kv v2 write over HTTP", floor: floorProposing, prepare: writes},
 		{name: "kv v2 read", floor: floorHTTP, goal: 0.85, clusterGoal: 0.7, profiled: true, prepare: reads},
+		{name: "kv v2 read by a fleet", floor: floorHTTP, prepare: fleetReads},
 		{name: "http alone", floor: floorPlain, prepare: health},
 		{name: "kv v2 mixed 95/5", floor: floorHTTP, prepare: mixed},
 		{name: "kv v2 cas contention", floor: floorRaft, prepare: contention},
@@ -186,29 +187,9 @@ func list(a *admin, conns int) (script, error) {
 	if a.err != nil {
 		return nil, a.err
 	}
-	at := func(i int) []byte {
-		return load.Message(http.MethodPost, fmt.Sprintf("/v1/%s/data/listed/%05d", path, i), a.target.token, value)
-	}
-	listed := a.target.names
-	each := (listed + conns - 1) / conns
-	fill, stop, err := callers(a.ctx, a.target, 0, conns, requests(func(conn, n int) []byte { return at((conn*each + n) % listed) }))
-	if err != nil {
-		return nil, err
-	}
-	defer stop()
-	failed := make(chan error, conns)
-	for _, w := range fill {
-		go func() {
-			var err error
-			for n := 0; n < each && err == nil; n++ {
-				err = w.Do(n)
-			}
-			failed <- err
-		}()
-	}
-	for range fill {
-		err = errors.Join(err, <-failed)
-	}
+	err := a.each(conns, a.target.names, func(c *load.Conn, i int) error {
+		return c.Do(load.Message(http.MethodPost, fmt.Sprintf("/v1/%s/data/listed/%05d", path, i), a.target.token, value), 0)
+	})
 	ask := load.Message("LIST", "/v1/"+path+"/metadata/listed", a.target.token, "")
 	return requests(func(int, int) []byte { return ask }), err
 }
