@@ -1,6 +1,8 @@
-// Package cache is a bounded map from bytes to values that is read without locks, for
-// what nearly every request asks for: sealed names, and rows of the state.
+// Package cache has maps that are bounded by the size of their values.
 //
-// It evicts by CLOCK (second chance), so that one long listing does not displace what is
-// asked for again and again.
+// A Cache is read without locks, for what nearly every request asks for: sealed names, and
+// rows of the state. It evicts by CLOCK (second chance), so that one long listing does not
+// displace what is asked for again and again.
+//
+// A Map is for what is derived from rows: tokens, identities and ACLs.
 package cache

@@ -92,6 +92,9 @@ type Info struct {
 	Sanitized map[string]any
 }
 
+// DefaultCallerBytes holds some thousand callers.
+const DefaultCallerBytes = 12 << 20
+
 // Config is what a Core is made of.
 type Config struct {
 	Node    Node
@@ -125,6 +128,9 @@ type Config struct {
 	IndexWait time.Duration
 	// LookEvery is how often a leader looks for what has fallen due; DefaultLookEvery if 0.
 	LookEvery time.Duration
+	// CallerBytes is the memory for the tokens, identities and ACLs of recent callers;
+	// DefaultCallerBytes if 0.
+	CallerBytes int
 	// Logs, if set, are what sys/loggers and sys/monitor work on.
 	Logs *logs.Hub
 }
@@ -207,6 +213,7 @@ func New(ctx context.Context, cfg Config) (*Core, error) {
 		cfg.IndexWait = DefaultIndexWait
 	}
 	cfg.LookEvery = cmp.Or(cfg.LookEvery, DefaultLookEvery)
+	cfg.CallerBytes = cmp.Or(cfg.CallerBytes, DefaultCallerBytes)
 	c := &Core{cfg: cfg, log: cfg.Logger}
 	c.Ceremonies, c.Membership, c.Snapshots = &Ceremonies{core: c}, &Membership{core: c}, &Snapshots{core: c}
 	c.ctx, c.cancel = context.WithCancel(ctx)

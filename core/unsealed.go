@@ -95,10 +95,11 @@ func newUnsealed(c *Core, keyring *seal.Keyring) (*Unsealed, error) {
 	mounted := func() *mounts.Mounts { return u.mounts }
 	u.quotas = quotas.New(mounted)
 	u.tokens = tokens.New(barrier, keyring.Derive(labelTokenIDs, 32), tokens.Deps{
-		Cubbyhole: u.emptyCubbyhole, Ways: u.way, Count: u.quotas.Take, Free: quotas.Free,
+		CacheBytes: c.cfg.CallerBytes / 10 * 4, Cubbyhole: u.emptyCubbyhole, Ways: u.way, Count: u.quotas.Take, Free: quotas.Free,
 		Gone: func(tx *state.Tx, key []byte) error { return u.issued.Gone(tx, key) },
 	})
-	u.policies, u.identity = policies.New(), identity.New()
+	// A caller's ACL is made in a tenth of the time that reading its identity takes.
+	u.policies, u.identity = policies.New(c.cfg.CallerBytes/10), identity.New(c.cfg.CallerBytes/10*5)
 	list := append([]*engines.Engine{tokens.Engine(u.tokens, u.policies.Missing, u.identity)}, c.cfg.Engines...)
 	u.issued = issued.New(issued.Deps{Mounts: mounted, Tokens: u.tokens, Entity: identity.EntityUsable, Log: u.log, MarkKey: keyring.Derive(labelMarks, 32), Count: u.quotas.Take, Free: quotas.Free, LookEvery: u.core.cfg.LookEvery})
 	u.mfa = mfa.New(mfa.Deps{Mounts: mounted, Identity: u.identity, Factors: c.cfg.Factors})

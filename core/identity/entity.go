@@ -78,7 +78,7 @@ func (e *engine) showEntity(tx *state.Tx, ent *Entity) (*engines.Response, error
 	if err != nil {
 		return nil, err
 	}
-	all, err := groupsOf(tx, ent.ID)
+	all, err := groupsOf(tx, ent.ID, groupByID)
 	if err != nil {
 		return nil, err
 	}

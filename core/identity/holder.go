@@ -3,15 +3,11 @@ package identity
 import (
 	"slices"
 	"strings"
-	"sync"
 	"sync/atomic"
 
 	"github.com/coffer-secrets/coffer/core/state"
 	"github.com/coffer-secrets/coffer/engines"
 )
-
-// maxHolders bounds how many callers are cached.
-const maxHolders = 1 << 14
 
 // Holder is what an entity comes to for a request: its policies, those of its
 // groups included, and what policies' templates are filled with. It is
@@ -27,22 +23,14 @@ type Holder struct {
 	Index uint64
 }
 
-// holders are what was derived from one state of the table.
-type holders struct {
-	index uint64
-	mu    sync.RWMutex
-	byID  map[string]*Holder
-	// byFactor are the aliases that logins were found by.
-	byFactor map[aliasFactor]*Alias
+// Identity gives callers their identity. It is safe for concurrent use.
+type Identity struct {
+	current    atomic.Pointer[holders]
+	cacheBytes int
 }
 
-type aliasFactor struct{ accessor, name string }
-
-// Identity gives callers their identity. It is safe for concurrent use.
-type Identity struct{ current atomic.Pointer[holders] }
-
-// New returns an identity with nothing cached.
-func New() *Identity { return new(Identity) }
+// New returns an identity with nothing cached, whose cache takes up to so many bytes.
+func New(cacheBytes int) *Identity { return &Identity{cacheBytes: cacheBytes} }
 
 // errGone is the answer to a token whose entity must not be used.
 func errGone() error { return engines.Errorf(engines.KindDenied, "permission denied") }
@@ -52,75 +40,8 @@ func (s *Identity) Holder(tx *state.Tx, id string) (*Holder, error) {
 	return s.at(tx.TableIndex(state.Identities)).holder(tx, id)
 }
 
-func (c *holders) holder(tx *state.Tx, id string) (*Holder, error) {
-	c.mu.RLock()
-	h := c.byID[id]
-	c.mu.RUnlock()
-	if h == nil || tx.Wrote(state.Identities) { // a login has just changed who is in which group
-		var err error
-		if h, err = derive(tx, id, c.index); err != nil {
-			return nil, err
-		}
-		if !tx.Wrote(state.Identities) { // else it may rest on what has not been committed
-			c.keep(id, h)
-		}
-	}
-	if h.Entity == nil || h.Entity.Disabled {
-		return nil, errGone()
-	}
-	return h, nil
-}
-
-func (c *holders) keep(id string, h *Holder) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(c.byID) >= maxHolders {
-		clear(c.byID)
-	}
-	c.byID[id] = h
-}
-
-// alias returns the alias that logins of a name at a mount are known by, nil if
-// there is none. It is shared: it must not be changed.
-func (c *holders) alias(tx *state.Tx, accessor, name string) (*Alias, error) {
-	key := aliasFactor{accessor, name}
-	c.mu.RLock()
-	a := c.byFactor[key]
-	c.mu.RUnlock()
-	if a != nil && !tx.Wrote(state.Identities) {
-		return a, nil
-	}
-	a, err := aliasByFactor(tx, aliasDir, aliasNameDir, accessor, name)
-	if err != nil || a == nil || tx.Wrote(state.Identities) {
-		return a, err
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(c.byFactor) >= maxHolders {
-		clear(c.byFactor)
-	}
-	c.byFactor[key] = a
-	return a, nil
-}
-
-func (s *Identity) at(index uint64) *holders {
-	for {
-		c := s.current.Load()
-		if c != nil && c.index == index {
-			return c
-		}
-		fresh := &holders{index: index, byID: make(map[string]*Holder), byFactor: make(map[aliasFactor]*Alias)}
-		if c != nil && c.index > index { // an older snapshot: derive for it alone
-			return fresh
-		}
-		if s.current.CompareAndSwap(c, fresh) {
-			return fresh
-		}
-	}
-}
-
-func derive(tx *state.Tx, id string, index uint64) (*Holder, error) {
-	h := &Holder{Index: index}
+func (c *holders) derive(tx *state.Tx, id string) (*Holder, error) {
+	h := &Holder{Index: c.index}
 	var err error
 	if h.Entity, err = entityByID(tx, id); err != nil || h.Entity == nil {
 		return h, err
@@ -134,7 +55,7 @@ func derive(tx *state.Tx, id string, index uint64) (*Holder, error) {
 			h.aliases = append(h.aliases, a)
 		}
 	}
-	if h.groups, err = groupsOf(tx, id); err != nil {
+	if h.groups, err = groupsOf(tx, id, c.group); err != nil {
 		return nil, err
 	}
 	h.Policies = slices.Clone(h.Entity.Policies)
@@ -143,12 +64,12 @@ func derive(tx *state.Tx, id string, index uint64) (*Holder, error) {
 		h.external = h.external || g.Type == externalGroup
 	}
 	slices.Sort(h.Policies)
-	h.Policies = slices.Compact(h.Policies)
+	h.Policies = slices.Clone(slices.Compact(h.Policies)) // without the room of the duplicates
 	return h, nil
 }
 
 // groupsOf lists the groups that an entity is in, directly or through others.
-func groupsOf(tx *state.Tx, entityID string) ([]*Group, error) {
+func groupsOf(tx *state.Tx, entityID string, byID func(*state.Tx, string) (*Group, error)) ([]*Group, error) {
 	seen := make(map[string]bool)
 	var list []*Group
 	next, err := parents(tx, entityKind, entityID)
@@ -162,7 +83,7 @@ func groupsOf(tx *state.Tx, entityID string) ([]*Group, error) {
 			continue
 		}
 		seen[id] = true
-		g, err := groupByID(tx, id)
+		g, err := byID(tx, id)
 		if err != nil {
 			return nil, err
 		}

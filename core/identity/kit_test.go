@@ -31,9 +31,9 @@ func trusting() *engines.Engine {
 }
 
 // started has the auth method mounted at auth/who/ and secrets at secret/.
-func started(t *testing.T) (s *kit.Server, accessor string) {
+func started(t *testing.T, more ...kit.Option) (s *kit.Server, accessor string) {
 	t.Helper()
-	s = kit.New(t, kit.Engines(trusting()))
+	s = kit.New(t, append(more, kit.Engines(trusting()))...)
 	s.Put("sys/auth/who", body{"type": "trusting"})
 	s.Mount("secret", "kv", nil)
 	return s, s.Get("sys/auth/who").Text("data", "accessor")

@@ -21,7 +21,7 @@ func GroupExists(tx *state.Tx, id string) (bool, error) {
 	return g != nil, err
 }
 
-// Groups are those that the entity is in, directly or through others.
+// Groups are those that the entity is in, directly or through others, without their members.
 func (h *Holder) Groups() []*Group { return h.groups }
 
 // GroupIDs are the ids of Groups.

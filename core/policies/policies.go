@@ -3,9 +3,7 @@ package policies
 import (
 	"encoding/json"
 	"slices"
-	"strconv"
 	"strings"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -16,7 +14,6 @@ import (
 
 const (
 	maxPolicyBytes = 512 << 10
-	maxCompiled    = 4096
 	aclDir         = "acl/"
 )
 
@@ -31,136 +28,18 @@ type Stored struct {
 }
 
 // Policies reads and writes policies. It is safe for concurrent use.
-type Policies struct{ compiled atomic.Pointer[compiled] }
-
-// compiled holds what was made of one state of the table.
-type compiled struct {
-	index uint64
-	mu    sync.RWMutex
-	acls  map[string]entry
+type Policies struct {
+	compiled atomic.Pointer[compiled]
+	// filledBytes bounds the memory for the ACLs of single callers.
+	filledBytes int
 }
 
-// entry is what a list of policies came to, until the first of them expires;
-// the zero time if none does.
-type entry struct {
-	acl   *policy.ACL
-	until time.Time
-	// templated says that the policies allow more to a caller with an identity.
-	templated bool
-	// missing are the names that no policy has.
-	missing []string
-}
-
-// Subject is the identity that the templates of policies are filled from.
-type Subject struct {
-	// ID and Index identify what Resolve gives.
-	ID      string
-	Index   uint64
-	Resolve policy.Resolver
-}
-
-// New returns policies with nothing compiled yet.
-func New() *Policies { return &Policies{} }
+// New returns policies with nothing compiled yet. The ACLs that it keeps for single callers
+// take up to so many bytes.
+func New(cacheBytes int) *Policies { return &Policies{filledBytes: cacheBytes} }
 
 func region(tx *state.Tx) *state.Region {
 	return tx.Region(state.Prefix(state.Policies, state.RootNamespace))
-}
-
-// ACL returns the compiled form of the policies with these names, which are
-// sorted, for a subject; nil for a caller without an identity. Names of policies
-// that do not exist allow nothing.
-func (p *Policies) ACL(tx *state.Tx, names []string, subject *Subject) (*policy.ACL, error) {
-	c := p.at(tx.TableIndex(state.Policies))
-	key := strings.Join(names, "\x00")
-	plain, err := p.entry(tx, c, key, names, nil)
-	if err != nil || !plain.templated || subject == nil {
-		return plain.acl, err
-	}
-	key += "\x01" + subject.ID + "\x01" + strconv.FormatUint(subject.Index, 16)
-	filled, err := p.entry(tx, c, key, names, subject.Resolve)
-	return filled.acl, err
-}
-
-// Missing returns those of the names that no policy has. They allow nothing,
-// which who wrote them may not know.
-func (p *Policies) Missing(tx *state.Tx, names []string) ([]string, error) {
-	e, err := p.entry(tx, p.at(tx.TableIndex(state.Policies)), strings.Join(names, "\x00"), names, nil)
-	return e.missing, err
-}
-
-// entry returns what is cached under a key, or makes it.
-func (p *Policies) entry(tx *state.Tx, c *compiled, key string, names []string, resolve policy.Resolver) (entry, error) {
-	c.mu.RLock()
-	known, ok := c.acls[key]
-	c.mu.RUnlock()
-	if ok && (known.until.IsZero() || tx.Now().Before(known.until)) {
-		return known, nil
-	}
-	made, err := p.compile(tx, names, resolve)
-	if err != nil || tx.Wrote(state.Policies) { // may rest on what this transaction has not committed
-		return made, err
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if len(c.acls) >= maxCompiled {
-		clear(c.acls)
-	}
-	c.acls[key] = made
-	return made, nil
-}
-
-func (p *Policies) at(index uint64) *compiled {
-	for {
-		c := p.compiled.Load()
-		if c != nil && c.index == index {
-			return c
-		}
-		fresh := &compiled{index: index, acls: make(map[string]entry)}
-		if c != nil && c.index > index { // an older snapshot: compile for it alone
-			return fresh
-		}
-		if p.compiled.CompareAndSwap(c, fresh) {
-			return fresh
-		}
-	}
-}
-
-func (p *Policies) compile(tx *state.Tx, names []string, resolve policy.Resolver) (entry, error) {
-	var list []*policy.Policy
-	var out entry
-	for _, name := range names {
-		if name == policy.Root {
-			list = append(list, policy.RootPolicy())
-			continue
-		}
-		if checkName(name) != nil {
-			continue // tokens may hold names that no policy can have
-		}
-		stored, err := p.Get(tx, name)
-		if err != nil {
-			return entry{}, err
-		}
-		if stored == nil {
-			out.missing = append(out.missing, name)
-			continue
-		}
-		if end := stored.Expiration; !end.IsZero() {
-			if !tx.Now().Before(end) {
-				continue
-			}
-			if out.until.IsZero() || end.Before(out.until) {
-				out.until = end
-			}
-		}
-		parsed, err := policy.Parse(name, stored.Text)
-		if err != nil {
-			return entry{}, engines.Internal(err) // was parsed when it was written
-		}
-		list = append(list, parsed)
-		out.templated = out.templated || parsed.Templated()
-	}
-	out.acl = policy.Compile(list, resolve)
-	return out, nil
 }
 
 // Get returns a policy, or nil if there is none of that name.

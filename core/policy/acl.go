@@ -1,7 +1,6 @@
 package policy
 
 import (
-	"maps"
 	"slices"
 	"strings"
 
@@ -13,6 +12,7 @@ import (
 type Rule struct {
 	pattern
 	grant
+	id string // the identity of the pattern
 	// Sources are the blocks that the rule was merged from.
 	Sources []Source
 }
@@ -33,61 +33,24 @@ func (r *Rule) Capabilities() Capability { return r.caps }
 
 // ACL is the compiled form of policies. It is immutable and safe for concurrent
 // use.
+//
+// An ACL is a layer of rules on top of another ACL, so that callers share what they have in
+// common. A rule of the layer includes, and hides, one for the same pattern below it.
 type ACL struct {
 	root bool
-	// exact are the rules without wildcards, prefixes those whose only wildcard
+	// base is the ACL below, or nil. given are the rules of this layer before they are merged
+	// with those of base.
+	base  *ACL
+	given ruleSet
+	// exact are the layer's rules without wildcards, prefixes those whose only wildcard
 	// is a '*' at the end, by what precedes it; segments are the others, the
 	// most specific first.
 	exact    map[string]*Rule
-	prefixes *radix.Tree
+	prefixes *radix.Node
 	segments []*Rule
-	folded   folded
-}
-
-// Compile merges policies. resolve fills templates; nil fills none, and a rule
-// whose templates cannot be filled is for no path.
-func Compile(list []*Policy, resolve Resolver) *ACL {
-	root := false
-	merged := make(map[string]*Rule)
-	for _, p := range list {
-		root = root || p.root
-		for i := range p.rules {
-			s := &p.rules[i]
-			pat, ok := fill(s.path, resolve)
-			if !ok {
-				continue
-			}
-			id := pat.identity()
-			rule := merged[id]
-			if rule == nil {
-				rule = &Rule{pattern: pat}
-				merged[id] = rule
-			}
-			rule.merge(s.grant)
-			rule.Sources = append(rule.Sources, Source{Policy: p.Name, Line: s.line, Path: s.written()})
-		}
-	}
-	a := arrange(merged)
-	a.root = root
-	return a
-}
-
-// arrange makes an ACL of rules whose patterns all differ.
-func arrange(merged map[string]*Rule) *ACL {
-	a := &ACL{exact: make(map[string]*Rule)}
-	tree := radix.New().Txn()
-	for _, rule := range merged {
-		if path, ok := rule.exact(); ok {
-			a.exact[path] = rule
-		} else if rule.plus == 0 {
-			tree.Insert([]byte(rule.literal()), rule)
-		} else {
-			a.segments = append(a.segments, rule)
-		}
-	}
-	a.prefixes = tree.Commit()
-	slices.SortFunc(a.segments, func(x, y *Rule) int { return y.order(&x.pattern) })
-	return a
+	// templates are those of all layers, until they are filled.
+	templates []*template
+	folded    folded
 }
 
 // identity is the same for patterns that match the same, however they came to
@@ -142,12 +105,22 @@ func (g *grant) merge(other grant) {
 func (a *ACL) IsRoot() bool { return a.root }
 
 // best returns the most specific rule for a path, or nil.
-func (a *ACL) best(path string) *Rule {
+func (a *ACL) best(path string) (found *Rule) {
+	for ; a != nil; a = a.base {
+		if rule := a.bestOfLayer(path); rule != nil && (found == nil || rule.order(&found.pattern) > 0) {
+			found = rule
+		}
+	}
+	return found
+}
+
+func (a *ACL) bestOfLayer(path string) *Rule {
 	if rule, ok := a.exact[path]; ok {
 		return rule
 	}
 	var found *Rule
-	if _, value, ok := a.prefixes.Root().LongestPrefix([]byte(path)); ok {
+	if a.prefixes != nil {
+		_, value, _ := a.prefixes.LongestPrefix([]byte(path))
 		found, _ = value.(*Rule)
 	}
 	for _, rule := range a.segments {
@@ -170,7 +143,7 @@ func (a *ACL) find(path string) *Rule {
 	if !folder || rule != nil && rule.caps&Deny != 0 {
 		return rule
 	}
-	if _, ok := a.exact[path]; ok {
+	if rule != nil && rule.isExact() {
 		return rule
 	}
 	named := a.best(bare)
@@ -180,7 +153,7 @@ func (a *ACL) find(path string) *Rule {
 	case rule == nil:
 		return named
 	}
-	if _, ok := a.exact[bare]; ok || named.order(&rule.pattern) > 0 {
+	if named.isExact() || named.order(&rule.pattern) > 0 {
 		return named
 	}
 	return rule
@@ -207,19 +180,38 @@ func (a *ACL) matching(path string) []*Rule {
 // rules visits every rule, in no order.
 func (a *ACL) rules() func(yield func(*Rule) bool) {
 	return func(yield func(*Rule) bool) {
-		for rule := range maps.Values(a.exact) {
-			if !yield(rule) {
+		for l := a; l != nil; l = l.base {
+			if !l.visitLayer(func(rule *Rule) bool { return a.hides(l, rule) || yield(rule) }) {
 				return
 			}
 		}
-		for _, rule := range a.segments {
-			if !yield(rule) {
-				return
-			}
+	}
+}
+
+// hides reports whether a layer above l has a rule for the same pattern as one of l.
+func (a *ACL) hides(l *ACL, rule *Rule) bool {
+	for ; a != l; a = a.base {
+		if a.given[rule.id] != nil {
+			return true
 		}
-		a.prefixes.Root().Walk(func(_ []byte, value any) bool {
+	}
+	return false
+}
+
+// visitLayer reports whether visit wanted more after every rule of the layer.
+func (a *ACL) visitLayer(visit func(*Rule) bool) (more bool) {
+	for _, rule := range a.exact {
+		if !visit(rule) {
+			return false
+		}
+	}
+	more = !slices.ContainsFunc(a.segments, func(rule *Rule) bool { return !visit(rule) })
+	if more && a.prefixes != nil {
+		a.prefixes.Walk(func(_ []byte, value any) bool {
 			rule, _ := value.(*Rule)
-			return !yield(rule)
+			more = visit(rule)
+			return !more
 		})
 	}
+	return more
 }

@@ -260,7 +260,8 @@ func (r *Rule) gives() bool { return r.caps != 0 && r.caps&Deny == 0 }
 // Resultant shows the rules in the form that Vault's page expects.
 func (a *ACL) Resultant() map[string]any {
 	exact, glob := make(map[string]any), make(map[string]any)
-	for rule := range a.rules() {
+	// "a/+/" and "a/+/*" have one place there, which the less specific takes.
+	for _, rule := range slices.SortedFunc(a.rules(), func(x, y *Rule) int { return y.order(&x.pattern) }) {
 		entry := map[string]any{"capabilities": rule.caps.Names()}
 		if _, ok := rule.exact(); ok {
 			exact[rule.Path()] = entry

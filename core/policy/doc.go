@@ -11,5 +11,7 @@
 //     denies listing it, unless a rule names the folder itself.
 //   - What a template is filled with is one literal piece of a segment: no
 //     character in it acts as a wildcard or begins a new segment.
+//   - An ACL that is made in layers, to share rules among callers, decides as one
+//     that is made of all their policies at once.
 //   - A decision comes with its reasons, made by the code that decides.
 package policy

@@ -1,6 +1,7 @@
 package policy
 
 import (
+	"maps"
 	"slices"
 	"strings"
 	"sync/atomic"
@@ -64,25 +65,21 @@ func (a *ACL) For(f Folds) *ACL {
 }
 
 func (a *ACL) fold(f Folds) *ACL {
-	rules := slices.Collect(a.rules())
-	if !slices.ContainsFunc(rules, func(r *Rule) bool { return r.folds(f) }) {
+	base := a.base
+	if base != nil {
+		base = base.For(f)
+	}
+	rules := slices.Collect(maps.Values(a.given))
+	if base == a.base && !slices.ContainsFunc(rules, func(r *Rule) bool { return r.folds(f) }) {
 		return a
 	}
 	// Every node merges in the same order.
 	slices.SortFunc(rules, func(x, y *Rule) int { return x.order(&y.pattern) })
-	merged := make(map[string]*Rule, len(rules))
+	var given ruleSet
 	for _, from := range rules {
-		pat := from.fold(f)
-		id := pat.identity()
-		rule := merged[id]
-		if rule == nil {
-			rule = &Rule{pattern: pat}
-			merged[id] = rule
-		}
-		rule.merge(from.grant)
-		rule.Sources = append(rule.Sources, from.Sources...)
+		given.add(from.fold(f), from.grant, from.Sources...)
 	}
-	return arrange(merged)
+	return layer(base, given)
 }
 
 // folds reports whether folding changes the pattern.

@@ -144,7 +144,9 @@ func (p *pattern) measure() {
 }
 
 // exact reports whether the pattern is one path, which it then returns.
-func (p *pattern) exact() (string, bool) { return p.literal(), !p.glob && p.plus == 0 }
+func (p *pattern) exact() (string, bool) { return p.literal(), p.isExact() }
+
+func (p *pattern) isExact() bool { return !p.glob && p.plus == 0 }
 
 // literal joins the segments; meaningful without segments that stand for any.
 func (p *pattern) literal() string {

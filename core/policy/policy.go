@@ -24,18 +24,15 @@ type Policy struct {
 // RootPolicy returns the policy that allows everything.
 func RootPolicy() *Policy { return &Policy{Name: Root, root: true} }
 
-// Templated reports whether a path of the policy depends on who the caller is.
-func (p *Policy) Templated() bool {
-	return slices.ContainsFunc(p.rules, func(s statement) bool {
-		return slices.ContainsFunc(s.path, func(part piece) bool { return part.template })
-	})
-}
-
 // statement is one path block as written.
 type statement struct {
 	path []piece
 	line int
 	grant
+}
+
+func (s *statement) templated() bool {
+	return slices.ContainsFunc(s.path, func(part piece) bool { return part.template })
 }
 
 // written is the path as it was written.

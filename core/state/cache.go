@@ -2,9 +2,9 @@ package state
 
 import (
 	"hash/maphash"
-	"sync"
 	"sync/atomic"
 
+	"github.com/coffer-secrets/coffer/cache"
 	"github.com/coffer-secrets/coffer/fsm/fsmpb"
 )
 
@@ -16,13 +16,7 @@ const cacheShards = 16
 // change. It is safe for concurrent use.
 type Cache[T any] struct {
 	seed   maphash.Seed
-	shards [cacheShards]cacheShard[T]
-	limit  int
-}
-
-type cacheShard[T any] struct {
-	mu   sync.RWMutex
-	rows map[string]*cached[T]
+	shards [cacheShards]*cache.Map[*cached[T]]
 }
 
 type cached[T any] struct {
@@ -32,9 +26,16 @@ type cached[T any] struct {
 	confirmed atomic.Uint64
 }
 
-// NewCache returns a cache of about limit rows.
+// decodedBytes estimates the memory that a cached row takes, by the size of its key and value.
+func decodedBytes(key, value []byte) int { return 256 + len(key) + len(value)*3/2 }
+
+// NewCache returns a cache of about so many bytes.
 func NewCache[T any](limit int) *Cache[T] {
-	return &Cache[T]{seed: maphash.MakeSeed(), limit: limit / cacheShards}
+	c := &Cache[T]{seed: maphash.MakeSeed()}
+	for i := range c.shards {
+		c.shards[i] = cache.NewMap[*cached[T]](limit / cacheShards)
+	}
+	return c
 }
 
 // Get returns the decoded row, or the zero value if it is not there, and makes
@@ -42,10 +43,8 @@ func NewCache[T any](limit int) *Cache[T] {
 // changed.
 func (c *Cache[T]) Get(tx *Tx, key []byte, decode func(row *Row) (T, error)) (T, error) {
 	var zero T
-	shard := &c.shards[maphash.Bytes(c.seed, key)%cacheShards]
-	shard.mu.RLock()
-	hit := shard.rows[string(key)]
-	shard.mu.RUnlock()
+	shard := c.shards[maphash.Bytes(c.seed, key)%cacheShards]
+	hit, _ := shard.GetBytes(key)
 	table := tx.TableIndex(Table(key[0]))
 	if hit != nil && hit.confirmed.Load() == table && !tx.Wrote(Table(key[0])) {
 		// The whole table is as it was when the version was read.
@@ -71,13 +70,8 @@ func (c *Cache[T]) Get(tx *Tx, key []byte, decode func(row *Row) (T, error)) (T,
 	if err != nil {
 		return zero, err
 	}
-	shard.mu.Lock()
-	defer shard.mu.Unlock()
-	if len(shard.rows) >= c.limit || shard.rows == nil {
-		shard.rows = make(map[string]*cached[T]) // start over: a miss costs one decode
-	}
 	made := &cached[T]{version: row.Version, value: value}
 	made.confirmed.Store(table)
-	shard.rows[string(key)] = made
+	shard.Put(string(key), made, decodedBytes(key, opened.Value))
 	return value, nil
 }

@@ -75,10 +75,10 @@ type indexes struct {
 	kept uint64
 }
 
-const maxCachedNodes, maxCachedParts = 1024, 512
+const nodeCacheBytes, partCacheBytes = 8 << 20, 4 << 20
 
 func newIndexes() indexes {
-	return indexes{nodes: NewCache[*pages.Node](maxCachedNodes), parts: NewCache[[]pages.Change](maxCachedParts)}
+	return indexes{nodes: NewCache[*pages.Node](nodeCacheBytes), parts: NewCache[[]pages.Change](partCacheBytes)}
 }
 
 // index is the order of the names of one folder, as a transaction sees it.

@@ -323,7 +323,7 @@ func TestRegionsAreApart(t *testing.T) {
 func TestCacheFollowsVersions(t *testing.T) {
 	t.Parallel()
 	s, _ := newStore(t)
-	cache := state.NewCache[string](64)
+	cache := state.NewCache[string](64 << 10)
 	decoded := 0
 	read := func() (value string) {
 		view(t, s, func(r *state.Region) error {
@@ -365,7 +365,7 @@ func TestCacheSeesOwnWrites(t *testing.T) {
 	t.Parallel()
 	s, _ := newStore(t)
 	put(t, s, "a", "1")
-	cache := state.NewCache[string](64)
+	cache := state.NewCache[string](64 << 10)
 	decode := func(row *state.Row) (string, error) { return string(row.Value), nil }
 	if _, err := s.Update(t.Context(), func(tx *state.Tx) error {
 		key, err := region(tx).Key("a")

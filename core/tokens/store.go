@@ -58,6 +58,8 @@ type Tokens struct {
 type Deps struct {
 	Cubbyhole Cubbyhole
 	Ways      Ways
+	// CacheBytes is the memory for decoded tokens.
+	CacheBytes int
 	// Count, if set, counts a token that is made at a path and will end, in a
 	// role or none, or refuses it; what it returns is given to Free when the
 	// token has ended, unless it is empty.
@@ -71,7 +73,7 @@ type Deps struct {
 // New returns the tokens of a state whose ids are hidden under idKey.
 func New(barrier *seal.Barrier, idKey []byte, deps Deps) *Tokens {
 	return &Tokens{
-		barrier: barrier, cache: state.NewCache[*Token](1 << 16), deps: deps,
+		barrier: barrier, cache: state.NewCache[*Token](deps.CacheBytes), deps: deps,
 		macs: sync.Pool{New: func() any { return &hasher{mac: hmac.New(sha256.New, idKey)} }},
 	}
 }

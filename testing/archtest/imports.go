@@ -36,7 +36,7 @@ var arrows = []arrow{
 	{from: "http", to: append([]string{"core/...", "seal", "fsm"}, contract...), own: true},
 	// The system's paths show who is locked out, and unlock them. Second factors have
 	// the passcodes that the engine for them has.
-	{from: "core", to: append([]string{"fsm", "fsm/fsmpb", "seal", "auth/lockout", "engines/passcodes", "crash"}, contract...), own: true},
+	{from: "core", to: append([]string{"fsm", "fsm/fsmpb", "seal", "cache", "auth/lockout", "engines/passcodes", "crash"}, contract...), own: true},
 	{from: "cluster", to: []string{"fsm", "fsm/fsmpb", "crash"}, own: true},
 	{from: "fsm", to: []string{"cache"}, own: true},
 	{from: "seal", to: []string{"cache", "charset/pemtext", "clouds/..."}, own: true},

@@ -66,6 +66,8 @@ type memory struct {
 	log int64
 	// bodies are those of all requests that are under way.
 	bodies int64
+	// callers holds the tokens, identities and ACLs of recent callers.
+	callers int64
 }
 
 // divide shares a limit out; 0 is for as much as suits the machine.
@@ -74,7 +76,7 @@ func divide(limit int64) memory {
 		limit = min(defaultMemory, max(leastMemory, available()*3/4))
 	}
 	heap := max(limit-fixedMemory, leastHeap)
-	return memory{heap: heap, cache: heap / 9, memTable: min(heap/12, 64<<20), log: min(heap/18, 64<<20), bodies: heap / 6}
+	return memory{heap: heap, cache: heap / 9, memTable: min(heap/12, 64<<20), log: min(heap/18, 64<<20), bodies: heap / 6, callers: heap / 6}
 }
 
 // leastWALBytes is that much of a log in raft-wal, which takes no memory. A follower that lacks

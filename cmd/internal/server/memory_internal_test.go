@@ -41,11 +41,11 @@ func TestDivide(t *testing.T) {
 	t.Parallel()
 	small, large := divide(leastMemory), divide(4<<30)
 	for _, m := range []memory{small, large, divide(0)} {
-		if m.heap < 32<<20 || m.cache+2*m.memTable+m.log+m.bodies > m.heap {
+		if m.heap < 32<<20 || m.cache+2*m.memTable+m.log+m.bodies+m.callers > m.heap {
 			t.Errorf("%+v", m)
 		}
 	}
-	if large.cache <= small.cache || large.bodies <= small.bodies {
+	if large.cache <= small.cache || large.bodies <= small.bodies || large.callers <= small.callers {
 		t.Errorf("%+v, %+v", small, large)
 	}
 }

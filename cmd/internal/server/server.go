@@ -248,7 +248,7 @@ func (s *Server) openCore(ctx context.Context) error {
 		Node: s.node, Engines: builtin.Engines(), Factors: factors.All(), Logger: s.log.Logger, Info: info, Wrapper: s.wrapper, Retired: s.retired,
 		Limits:     mounts.Limits{Default: s.cfg.DefaultLeaseTTL, Max: s.cfg.MaxLeaseTTL},
 		RawStorage: s.cfg.RawStorage, Metrics: s.metrics.text, Reload: s.reloadPart, Audit: auditConfig(s.cfg),
-		Logs: s.log.hub, Peers: s.peers, Joiner: joiner{s.peers}, Members: s.node,
+		Logs: s.log.hub, Peers: s.peers, Joiner: joiner{s.peers}, Members: s.node, CallerBytes: int(divide(s.cfg.MemoryLimit).callers),
 	})
 	if err != nil {
 		return err
