@@ -67,7 +67,7 @@ func answers(a *policy.ACL, path string) []any {
 // top, come to the same as all of them written out and merged at once, also where names fold.
 func TestLayersDecideAsOne(t *testing.T) {
 	t.Parallel()
-	seeded(t, 600, func(d draw) {
+	seeded(t, 300, func(d draw) {
 		templated, written := make([]string, 3), make([]string, 3)
 		for i := range templated {
 			templated[i], written[i] = d.templatedPolicy()

@@ -49,14 +49,14 @@ func sustain(ctx context.Context, o options, w work, server *target, out io.Writ
 	}
 	defer stop()
 	pace := load.Pace{For: o.sustain / sustainParts, Rate: o.rate}
-	for part := range time.Duration(sustainParts) {
+	for part := range sustainParts {
 		c := crew{workers: list, pid: server.pid}
 		if err := c.round(ctx, pace, false, 0); err != nil {
 			return err
 		}
 		got := c.rounds[0]
 		each := c.used / time.Duration(max(1, len(got.Took)-got.Late))
-		if _, err := fmt.Fprintf(out, "%-24s %8s %9.0f %9s %9s %9s %4d MB %7d\n", w.name, (part+1)*pace.For, got.Rate,
+		if _, err := fmt.Fprintf(out, "%-24s %8s %9.0f %9s %9s %9s %4d MB %7d\n", w.name, time.Duration(part+1)*pace.For, got.Rate,
 			short(got.Quantile(0.5)), short(got.Quantile(0.99)), each.Round(time.Microsecond), c.memory>>20, got.Errors); err != nil {
 			return err
 		}
