@@ -3,9 +3,6 @@
 # testing/tools.
 version: "2"
 
-run:
-  timeout: 10m
-
 linters:
   default: none
   enable:
